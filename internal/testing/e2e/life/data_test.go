@@ -321,12 +321,22 @@ func (l *life) pass(command string) {
 		l.Save("rotator", name+".yaml", fmt.Sprintf("version: 1\nkeyset: %s\nstores: [{name: files, path: ../shop/%s, writers: [shop]}]\ntransient: [%s]\n", pattern, name, appClient))
 		l.await(commandsWork, func() error {
 			j := l.try("rotator", inventoryFile.ReplaceAllString(command, "--stores "+name+".yaml"))
-			if j.exitCode == exit.Partial && slices.ContainsFunc(l.suspended(), l.lacksQuorum) {
-				return nil
+			if j.failedOnly(l.undecidable()...) {
+				return nil // no such pass permits a destruction
 			}
 			return j.err
 		})
 	}
+}
+
+// undecidable returns what a pass says of the keysets of which it cannot tell whether they are disabled.
+func (m *model) undecidable() (texts []string) {
+	for _, word := range m.suspended() {
+		if m.lacksQuorum(word) {
+			texts = append(texts, nameOf(word)+": quorum unavailable: it is disabled on some members")
+		}
+	}
+	return texts
 }
 
 const rotationPage, rotationHeading = "rotation.md", "## Rotate once by hand"

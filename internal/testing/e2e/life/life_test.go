@@ -84,6 +84,9 @@ var givenLives = map[string]string{
 	"restored wait from before a reshare":       "install:tenants:tae3:following yearly backup:n1 grow restore:n1:older",
 	"restore late in a period":                  "install:tenants:unattended weeks restore:n2:fresh weeks",
 	"restored deleter beside an added node":     "install:orders:following erase:t2:30d backup:n4 add restore:n3:fresh elapse:t2:operators restore:n4:older",
+	"restart beside a leftover keyset":          "install:orders:following signup:t3 erase:t2:30d backup:n2 elapse:t2:operators restore:n2:older erase:t1:30d stop:n2 start:n2",
+	"outdated share among later members":        "install:tenants:tae3 backup:n1 refresh yearly grow grow restore:n1:older refresh",
+	"deletion that a restore has forgotten":     "install:orders:tae3:following backup:n1 signup:t3 erase:t3:30d elapse:t3:operators restore:n1:older elapse:t3:follower",
 	"higher threshold after a sign-up":          "install:tenants:tae3 grow add signup:t4 grow",
 }
 
@@ -100,6 +103,7 @@ var costlyLives = []string{
 	"leaver with only a disabled tenant", "leaver with only a leaving tenant", "restored wait of a suspended tenant", "restored wait of a leaving tenant",
 	"eviction beside a restored wait", "member that joined after a leaver", "follower of restored deleters", "higher threshold after a sign-up",
 	"restores during unattended rotation", "restored wait from before a reshare", "restore late in a period", "restored deleter beside an added node",
+	"restart beside a leftover keyset", "outdated share among later members", "deletion that a restore has forgotten",
 }
 
 func TestLife(t *testing.T) {

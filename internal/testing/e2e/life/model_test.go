@@ -25,6 +25,9 @@ type model struct {
 	unattended bool
 	// waiting is set if every member is known to have an unattended wait for each old epoch of overtakenTenant, and there is one.
 	waiting bool
+	// unacknowledged is set if a usage record was lost since the last resize. A reshare then clears the witnesses,
+	// which blocks the wait that would overtake it.
+	unacknowledged bool
 	// threshold is that of the tae3 keysets and of all new ones, and also access_approvals.
 	threshold int
 	// resized says what the last step that grew or shrank the cluster has changed.
@@ -273,9 +276,13 @@ func (m *model) add() {
 // mayResize reports whether the operators can follow the guide to growing and shrinking.
 func (m *model) mayResize() bool { return m.suites != onlyTAE1 && m.down == "" }
 
-// orOvertaken adds to each option of a change of members the one in which a wait ends after the proposal.
+// orOvertaken adds to each option of a reshare the one in which a wait ends after the proposal.
 func (m *model) orOvertaken(options []string) []string {
-	return slices.Concat(options, m.overtaken(options))
+	return slices.Concat(options, m.overtakenReshares(options))
+}
+
+func (m *model) overtakenReshares(options []string) []string {
+	return when(!m.unacknowledged, m.overtaken(options))
 }
 
 func (m *model) overtaken(options []string) (variants []string) {
@@ -348,8 +355,8 @@ func (k *keyset) loseMember(node string) {
 	k.exposed = k.exposed || remains && slices.Contains(k.members, node)
 }
 
-// oweDeletions has a follower's operator repeat the awaited deletions, since that node would serve
-// the epochs that a former member had.
+// oweDeletions has a follower's operator repeat the awaited deletions, as "If a keyset is disabled" in
+// docs/incidents.md says. That node would serve the epochs that a former member had.
 func (m *model) oweDeletions() {
 	for _, word := range m.in(awaitsDeletion) {
 		if k := m.keysets[word]; k.follower != "" {
@@ -374,6 +381,7 @@ func (m *model) reshare() {
 	before := m.threshold
 	m.threshold = (len(m.nodes) + 1) / 2
 	m.resized.threshold = m.threshold != before
+	m.unacknowledged = false
 	for _, k := range m.keysets {
 		if k.tae3 {
 			k.members = slices.Clone(m.nodes)
@@ -481,6 +489,7 @@ func (m *model) restore(node string, older bool) {
 	for _, k := range m.keysets {
 		k.restored = k.restored || slices.Contains(k.lagging, node)
 	}
+	m.unacknowledged = true
 	delete(m.kept, node)
 	m.outdated, m.beforeEviction = without(m.outdated, node), without(m.beforeEviction, node)
 	m.down = ""
@@ -508,6 +517,7 @@ func (m *model) replace(old string) {
 		k.loseMember(old)
 		k.members = append(without(k.members, old), successor)
 	}
+	m.unacknowledged = true
 	delete(m.owed, old)
 	delete(m.kept, old)
 	m.oweDeletions()

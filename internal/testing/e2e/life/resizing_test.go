@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -38,7 +37,6 @@ func (l *life) setApprovals(nodes []string) {
 		l.stopNode(node)
 		l.startNodes(node)
 		l.await(commandsWork, func() error { return probe(l.ops[node]) })
-		l.resumeWaits(node)
 	}
 	l.monitor.close(nodeIsDown, signUpClient)
 }
@@ -140,9 +138,6 @@ func (l *life) overtakeReshare(args []string, heading, proposer, flags string) (
 	if !isOvertaken(args) {
 		return nil
 	}
-	if l.lostRecords > 0 { // the reshare ends the witnesses that have stood in for those records
-		l.acknowledge(without(l.founders(), l.resized.newcomer)...)
-	}
 	l.overtake(func() {
 		first = l.try(proposer, l.page(resizingPage, heading, "keyset reshare", flags, l.termsFlags(), "--dir", "--no-wait --json --dir"))
 		l.require(commandsWork, first.err)
@@ -169,7 +164,6 @@ func (m *model) termsFlags() string {
 
 // reshareAll has one operator propose, and the others accept until that command returns.
 func (l *life) reshareAll(heading, verb, proposer string, terms ...string) *job {
-	l.destroyUnwitnessed()
 	proposal := l.begin(proposer, l.page(resizingPage, heading, verb, append(terms, "--dir", "--json --dir")...))
 	accept := l.page(resizingPage, heading, "keyset accept", append(terms, "--from n1", "--from "+proposer)...)
 	l.await(commandsWork, func() error {
@@ -178,10 +172,8 @@ func (l *life) reshareAll(heading, verb, proposer string, terms ...string) *job 
 		}
 		return errors.Join(errors.New("the proposer still waits"), failures(l.together(l.asked(), accept)))
 	})
-	if leftOut := proposal.exitCode == exit.Partial && len(l.suspended()) > 0; !leftOut {
-		l.require(commandsWork, proposal.err)
-	}
-	l.app.runReplica() // people take longer over the next step than this test
+	l.require(commandsWork, proposal.err)
+	l.app.runReplica() // a new client must find the keysets before the guide's next step too
 	return proposal
 }
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -162,11 +163,13 @@ func (l *life) begin(machine, script string) *job {
 	return j
 }
 
+var errorPrefix = regexp.MustCompile(`(?m)^tae-(node|client): `)
+
 // failedKeysets returns the lines with which a command that has exited with 20 reports its failures.
 func (j *job) failedKeysets() []string {
-	_, message, _ := strings.CutLast("\n"+string(j.stderr), "\ntae-node: ")
-	lines := strings.Split(strings.TrimSpace(message), "\n")
-	return slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, " failed:") })
+	parts := errorPrefix.Split(string(j.stderr), -1)
+	lines := strings.Split(strings.TrimSpace(parts[len(parts)-1]), "\n")
+	return slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, ":") }) // a heading
 }
 
 // failedOnly reports whether a command has exited with 20, and each of its failures has one of some texts.

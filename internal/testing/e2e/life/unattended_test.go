@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -83,8 +84,26 @@ func (l *life) keepSchedule() {
 func (l *life) passUntil(check func() error) {
 	l.await(scheduleProceeds, func() error {
 		l.routinePass(nil)
-		return check()
+		err := check()
+		if err != nil && l.mayLackWitnesses() {
+			l.acknowledgeIfAdvised()
+		}
+		return err
 	})
+}
+
+// acknowledgeIfAdvised follows only this advice of the doctors, since any other would hide that the schedule has stopped.
+func (l *life) acknowledgeIfAdvised() {
+	acknowledges := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset acknowledge ") }
+	for _, j := range l.together(l.running(), "tae-node doctor --json --dir node") {
+		for _, f := range l.findings(j) {
+			if slices.ContainsFunc(f.Remedies, func(r admin.Remedy) bool { return slices.ContainsFunc(r.Commands, acknowledges) }) {
+				l.Logf("following the advice: acknowledge; %s", f.Text)
+				l.acknowledge(l.running()...)
+				return
+			}
+		}
+	}
 }
 
 // overtake lets a wait end after the proposal of a change, and before the other operators approve it. Every

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/usage"
@@ -97,7 +95,7 @@ func (l *life) elapse(args []string) {
 			return
 		}
 		if word != allEpochs && l.keysets[word].forgotten {
-			l.endWaits(due, atOnce)
+			l.outlastPostponed(due)
 			continue
 		}
 		l.await(waitsProceed, func() error { return l.stalled(due) })
@@ -115,6 +113,17 @@ func (l *life) endWaits(due []epoch, flags string) {
 		l.runAll(before[e].waiting(), e.command()+flags)
 	}
 	l.await(ordersAreFollowed, func() error { return l.unfollowed(due, before) })
+}
+
+// outlastPostponed shortens postponed waits until they are overdue. The doctors must then offer the command that ends them.
+func (l *life) outlastPostponed(due []epoch) {
+	before := l.erasures(l.nodes)
+	for _, e := range due {
+		l.runAll(before[e].waiting(), e.command()+shortly)
+	}
+	l.upset = true
+	o := newOperators(l)
+	l.await(adviceHeals, func() error { return errors.Join(o.consult(l.nodes, true), l.unfollowed(due, before)) })
 }
 
 // standsFor reports whether the word of a step covers an epoch. The epochs of an erased or suspended keyset
@@ -196,52 +205,11 @@ func (l *life) repeatDestructions(node string) {
 		missed := slices.Contains(state.holders, node) && state.waits[node] == nil
 		if e.number > 0 && missed && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
 			j := l.try(node, e.command()+" --after 30d")
-			if j.exitCode != exit.Partial || l.standsFor(allEpochs, e) {
+			if l.standsFor(allEpochs, e) || !j.failedOnly("the keyset is disabled") {
 				l.require(commandsWork, j.err)
 			}
 		}
 	}
-}
-
-// destroyUnwitnessed follows what `keyset list` says of a restored node's outdated share, which would block a
-// reshare. Doctor offers no command if fewer than t members have had and destroyed that epoch.
-func (l *life) destroyUnwitnessed() {
-	wait := " --after 2s"
-	if l.longWaits {
-		wait = " --after 7d"
-	}
-	states := l.erasures(l.running())
-	thresholds := map[string]int{} // the model already has that of the coming reshare
-	l.require(commandsWork, l.everyEpoch(l.running(), func(_ string, k admin.KeysetInfo) error {
-		thresholds[k.Name] = max(thresholds[k.Name], k.T)
-		return nil
-	}))
-	l.require(commandsWork, l.everyEpoch(l.running(), func(node string, k admin.KeysetInfo) error {
-		e := epoch{k.Name, k.Epoch}
-		unordered := k.Destruction == nil && strings.Contains(k.State, "or destroy the epoch if the other members have")
-		if state := states[e]; unordered && state != nil && state.begun && len(state.erasers) < thresholds[k.Name] {
-			l.Logf("following the advice of keyset list on %s: destroy %v", node, e)
-			return l.try(node, e.command()+wait).err
-		}
-		return nil
-	}))
-}
-
-// resumeWaits orders again the deletions that a restart has held on a restored node that has a leftover keyset. Nobody can
-// confirm that keyset, so the directory still counts as restored.
-func (l *life) resumeWaits(node string) {
-	keepsLeftover := func(word string) bool {
-		return l.keysets[word].restored && slices.Contains(l.keysets[word].lagging, node)
-	}
-	if !slices.ContainsFunc(l.leftover(), keepsLeftover) {
-		return
-	}
-	l.require(commandsWork, l.everyEpoch([]string{node}, func(_ string, k admin.KeysetInfo) error {
-		if d := k.Deletion; d != nil && d.State == admin.DestructionHeld && strings.Contains(d.Reason, "directory was restored") {
-			return l.try(node, d.Command+" --dir node").err
-		}
-		return nil
-	}))
 }
 
 type epochs []epoch
