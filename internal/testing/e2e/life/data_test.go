@@ -34,11 +34,16 @@ func (l *life) giveClusterFile(machines ...string) {
 	const page, heading = "operations/clients.md", "## Give a client the cluster file"
 	operator := l.founders()[0]
 	l.run(operator, "cp ../repository/access.yaml .")
-	export := l.page(page, heading, "access export")
-	if l.down != "" { // the command names that node, and the operator goes on
-		export = strings.Replace(export, "\n", " || test $? = 1\n", 1)
-	}
-	l.insist(commandsWork, operator, export)
+	status, export, _ := strings.Cut(l.page(page, heading, "access export"), "\n")
+	l.await(commandsWork, func() error {
+		j := l.try(operator, status)
+		_, obstacles, _ := strings.Cut(string(j.stderr), " is not complete: ")
+		if l.down != "" && strings.HasPrefix(obstacles, l.down+" is ") && !strings.Contains(obstacles, "; ") {
+			return nil // the guide lets the operator go on
+		}
+		return j.err
+	})
+	l.run(operator, export)
 	l.runAll(machines, fmt.Sprintf("cp ../%s/next.yaml .\n", operator)+l.page(page, heading, "mv next.yaml"))
 }
 
