@@ -1,5 +1,5 @@
 # The accepted breaks of programs that were written for the previous release. Each needs a gain for users,
-# and an upgrade step in CHANGELOG.md. breaks.go explains the fields, and .ci/record-release empties the list.
+# and a step in the upgrade guide. breaks.go explains the fields, and .ci/record-release empties the list.
 
 - reason: The hidden flag --token-version accepted only its default, for the scripts of 0.17.0.
   scripts:
@@ -9,7 +9,7 @@
 
 - reason: Keyset.Rotate fails an object that fewer than 2t-1 nodes have confirmed. It kept a copy instead, which nobody checked, while a faulty node could spoil the object.
 
-- reason: A stream uses several cores if one end is a file or a pipe, and otherwise takes turns. file_format decided that, so the default was slow, and the setting unsafe on one connection.
+- reason: A stream uses several cores if one end is a file or a pipe, and otherwise takes turns. file_format decided that, so the default was slow, and the setting unsafe on one connection. A Reader that has read ahead cannot continue after a failed io.Copy.
 
 - reason: A rotated file keeps its age, since a cleanup deleted newer backups in its place. A mirror that compares with the time of its last copy needs --new-times.
 
@@ -28,7 +28,7 @@
       line: "exec sh -c 'echo | tae-client encrypt -o dump.tae'"
       instead: "exec sh -c 'echo | tae-client encrypt -o dump.tae.new && mv dump.tae.new dump.tae'"
 
-- reason: A tree kept outputs of another keyset, mode or associated data, and outputs that could not be restored together.
+- reason: A tree kept outputs of another keyset, mode or associated data, outputs of a closed or destroyed epoch, and outputs that could not be restored together.
   scripts:
     - script: tree.txt
       line: exec tae-client encrypt --skip-existing --json --output-dir out in
@@ -38,7 +38,7 @@
 
 - reason: A URL in the place of a path named a local directory, so that objects and plaintext never reached their bucket.
 
-- reason: keyset destroy closed an epoch after one of its objects was rotated, and with a writer that no report covered. It now needs clean reports that cover every writer.
+- reason: keyset destroy closed an epoch after one of its objects was rotated, and with a writer that no report covered. It now needs clean reports that cover every writer, and an acknowledgement if the nodes may have forgotten one.
   scripts:
     - script: whole-object.txt
       line: "\ttae-node keyset destroy default --epoch 1 --yes --dir $node"
@@ -136,4 +136,6 @@
       line: "stderr 'first run `tae-node cluster set-min-threshold 3`'"
       instead: ""
 
-- reason: dot refuses a column of IDs, and under --scale a first row that may have a decimal comma. It gave wrong products for both.
+- reason: dot refuses a column of IDs, and under --scale a first row that may have a decimal comma. It gave wrong products for both. Below a header of one cell, compute no longer splits a row at its commas.
+
+- reason: The JSON field changed_since of an exposure is gone. It told which member could propose a new epoch, and every member now can.
