@@ -56,7 +56,8 @@ func (w *Writer) Confirm(code string) error {
 		for keyset, r := range w.records {
 			r = r.clone()
 			for i, f := range r.Files {
-				if f.State == admin.FileArchived && f.Recipients != w.to.id {
+				listed := f.State == admin.FileArchived || f.State == admin.FileLive // a restored node may archive that as it is
+				if listed && f.Recipients != w.to.id {
 					r.Files[i].Opened = opened
 				}
 			}

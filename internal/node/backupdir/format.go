@@ -126,7 +126,7 @@ type NodeFile struct {
 	Configuration
 	Recipients []string `json:"recipients"`
 	Code       string   `json:"code"` // for `backup confirm`
-	// FullCode also confirms that all archived epochs open, whatever their recipients.
+	// FullCode also confirms that all listed epochs open, whatever their recipients.
 	FullCode string `json:"full_code,omitempty"`
 	// Lists has each list's lowest valid sequence number, by keyset ID in hexadecimal.
 	Lists map[string]uint64 `json:"lists"`

@@ -73,7 +73,7 @@ type file struct {
 	Recipients string          `json:"recipients"` // empty if unknown
 	Sum        string          `json:"sum"`        // of the encrypted file
 	Damaged    bool            `json:"damaged,omitempty"`
-	// Opened is the code with whose confirmation the operator has opened this archived file.
+	// Opened is the code with whose confirmation the operator has opened this file.
 	Opened string `json:"opened,omitempty"`
 
 	Needed    bool   `json:"needed,omitempty"` // the archive, when the node last looked

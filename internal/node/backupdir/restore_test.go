@@ -1,6 +1,7 @@
 package backupdir
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 )
@@ -64,5 +66,27 @@ func TestRestoredNodeKnowsItsLists(t *testing.T) {
 	r, err := load[record](installed(t, s.Copy), recordName(s.first.Keyset))
 	if want := sum(s.files[listName(s.first.Keyset)].Data); err != nil || r.ListSum != want {
 		t.Errorf("got %q, %v, want %q", r.ListSum, err, want)
+	}
+}
+
+// A node that is restored from before a destruction archives that epoch's file without writing it again.
+func TestFullCodeCoversLiveFilesOfARestore(t *testing.T) {
+	for full, want := range map[bool]admin.KeyState{true: admin.KeyConfirmed, false: admin.KeyEarlier} {
+		s := newShipment(t)
+		c := s.open()
+		c.KeepCode = true
+		w, err := New(Config{Key: s.key, Sealer: installed(t, c), Settings: config.Backup{Dir: "d", Recipients: c.Node.Recipients}, Wall: time.Now})
+		must(t, err)
+		code := c.Node.Code
+		if full {
+			code = c.CodeForRestore(c.Verify())
+		}
+		must(t, w.Confirm(code))
+
+		files := w.Files()
+		live := slices.IndexFunc(files, func(f admin.BackupFile) bool { return f.State == admin.FileLive })
+		if live < 0 || files[live].Key != want {
+			t.Errorf("full code %v: got %+v, want a live file with the key %v", full, files, want)
+		}
 	}
 }
