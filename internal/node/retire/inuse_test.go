@@ -184,6 +184,7 @@ func TestJudgeUse(t *testing.T) {
 		"two members lack the epoch":      {steps{lacksFirst(1), lacksFirst(2)}, "unvisited [1] [app]"},
 		"all others do":                   {steps{lacksFirst(1), lacksFirst(2), lacksFirst(3)}, ""},
 		"this node waits":                 {steps{waits(0, waitRuns)}, ""},
+		"also after ignoring the stores":  {steps{waits(0, waitRuns, 1)}, ""},
 		"t others wait":                   {steps{waits(1, waitRuns), waits(2, waitRuns)}, ""},
 		"one other waits":                 {steps{waits(1, waitRuns)}, "unvisited [1] [app]"},
 		"they have ignored the stores":    {steps{waits(1, waitRuns, 1), waits(2, waitRuns, 1)}, "unvisited [1] [app]"},
