@@ -87,6 +87,8 @@ var givenLives = map[string]string{
 	"restart beside a leftover keyset":          "install:orders:following signup:t3 erase:t2:30d backup:n2 elapse:t2:operators restore:n2:older erase:t1:30d stop:n2 start:n2",
 	"outdated share among later members":        "install:tenants:tae3 backup:n1 refresh yearly grow grow restore:n1:older refresh",
 	"deletion that a restore has forgotten":     "install:orders:tae3:following backup:n1 signup:t3 erase:t3:30d elapse:t3:operators restore:n1:older elapse:t3:follower",
+	"restore from before a replacement":         "install:orders:following yearly backup:n3 replace:n1:lost restore:n3:older",
+	"shortened wait of a new member":            "install:orders:tae3:following late:n3 erase:t2:30d grow shrink:n2 yearly grow grow shrink:n3 grow",
 	"higher threshold after a sign-up":          "install:tenants:tae3 grow add signup:t4 grow",
 }
 
@@ -104,6 +106,7 @@ var costlyLives = []string{
 	"eviction beside a restored wait", "member that joined after a leaver", "follower of restored deleters", "higher threshold after a sign-up",
 	"restores during unattended rotation", "restored wait from before a reshare", "restore late in a period", "restored deleter beside an added node",
 	"restart beside a leftover keyset", "outdated share among later members", "deletion that a restore has forgotten",
+	"restore from before a replacement", "shortened wait of a new member",
 }
 
 func TestLife(t *testing.T) {
