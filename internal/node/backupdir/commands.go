@@ -43,7 +43,7 @@ func (w *Writer) Archive(id keygen.ID, unattended bool, erase func() error) erro
 }
 
 // Confirm records that an operator has decrypted the node file, which has this code. The full
-// code also vouches for the archived files that were written for other or unknown recipients.
+// code also vouches for the listed files that were written for other or unknown recipients.
 func (w *Writer) Confirm(code string) error {
 	given := []byte(strings.ToLower(strings.TrimSpace(code)))
 	return w.inTurn(func() error {
