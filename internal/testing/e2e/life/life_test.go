@@ -89,6 +89,7 @@ var givenLives = map[string]string{
 	"deletion that a restore has forgotten":     "install:orders:tae3:following backup:n1 signup:t3 erase:t3:30d elapse:t3:operators restore:n1:older elapse:t3:follower",
 	"restore from before a replacement":         "install:orders:following yearly backup:n3 replace:n1:lost restore:n3:older",
 	"shortened wait of a new member":            "install:orders:tae3:following late:n3 erase:t2:30d grow shrink:n2 yearly grow grow shrink:n3 grow",
+	"eviction beside an interrupted wait":       "install:tenants:tae3:following erase:t2:30d yearly yearly grow restore:n2:fresh shrink:n4",
 	"higher threshold after a sign-up":          "install:tenants:tae3 grow add signup:t4 grow",
 }
 
@@ -106,7 +107,7 @@ var costlyLives = []string{
 	"eviction beside a restored wait", "member that joined after a leaver", "follower of restored deleters", "higher threshold after a sign-up",
 	"restores during unattended rotation", "restored wait from before a reshare", "restore late in a period", "restored deleter beside an added node",
 	"restart beside a leftover keyset", "outdated share among later members", "deletion that a restore has forgotten",
-	"restore from before a replacement", "shortened wait of a new member",
+	"restore from before a replacement", "shortened wait of a new member", "eviction beside an interrupted wait",
 }
 
 func TestLife(t *testing.T) {
