@@ -169,7 +169,10 @@ var errorPrefix = regexp.MustCompile(`(?m)^tae-(node|client): `)
 func (j *job) failedKeysets() []string {
 	parts := errorPrefix.Split(string(j.stderr), -1)
 	lines := strings.Split(strings.TrimSpace(parts[len(parts)-1]), "\n")
-	return slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, ":") }) // a heading
+	if len(lines) > 1 && strings.HasSuffix(lines[0], ":") { // a heading
+		return lines[1:]
+	}
+	return lines
 }
 
 // failedOnly reports whether a command has exited with 20, and each of its failures has one of some texts.

@@ -108,19 +108,22 @@ func (l *life) elapse(args []string) {
 
 // endWaits returns once the nodes that had a wait have erased the keys, and the other holders follow them.
 func (l *life) endWaits(due []epoch, flags string) {
+	before := l.shortenWaits(due, flags)
+	l.await(ordersAreFollowed, func() error { return l.unfollowed(due, before) })
+}
+
+// shortenWaits repeats each waiting node's order with flags, and returns the state from before that.
+func (l *life) shortenWaits(due []epoch, flags string) map[epoch]*erasure {
 	before := l.erasures(l.nodes)
 	for _, e := range due {
 		l.runAll(before[e].waiting(), e.command()+flags)
 	}
-	l.await(ordersAreFollowed, func() error { return l.unfollowed(due, before) })
+	return before
 }
 
 // outlastPostponed shortens postponed waits until they are overdue. The doctors must then offer the command that ends them.
 func (l *life) outlastPostponed(due []epoch) {
-	before := l.erasures(l.nodes)
-	for _, e := range due {
-		l.runAll(before[e].waiting(), e.command()+shortly)
-	}
+	before := l.shortenWaits(due, shortly)
 	l.upset = true
 	o := newOperators(l)
 	l.await(adviceHeals, func() error { return errors.Join(o.consult(l.nodes, true), l.unfollowed(due, before)) })
@@ -205,7 +208,7 @@ func (l *life) repeatDestructions(node string) {
 		missed := slices.Contains(state.holders, node) && state.waits[node] == nil
 		if e.number > 0 && missed && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
 			j := l.try(node, e.command()+" --after 30d")
-			if l.standsFor(allEpochs, e) || !j.failedOnly("the keyset is disabled") {
+			if l.standsFor(allEpochs, e) || !j.failedOnly("the keyset is disabled", "to the keyset's deletion") {
 				l.require(commandsWork, j.err)
 			}
 		}
