@@ -22,6 +22,8 @@ type selectedEpochs struct {
 	overridden []uint16 // those whose order, which --held restarts, had --ignore-stores
 	use        admin.EpochUse
 	unfinished error // why destroying them is not enough
+
+	endsByDeletion bool // the eviction's only step here is to wait for the keyset's deletion
 }
 
 // IsPattern reports whether an argument stands for any number of keysets.
@@ -131,6 +133,8 @@ func (d Destruction) selectExposed(ctx context.Context, own []admin.KeysetInfo) 
 		return nil, err
 	}
 
+	rows := rowsByName(own)
+	hasDeletion := func(k admin.KeysetInfo) bool { return k.Deletion != nil }
 	for _, k := range e.Keysets {
 		if EndsByDeletion(k, deleted) {
 			cli.Warnf(d.Terminal.Out, "left out %s, which other members have deleted, and whose deletion is scheduled here; "+
@@ -139,7 +143,10 @@ func (d Destruction) selectExposed(ctx context.Context, own []admin.KeysetInfo) 
 		}
 		use := k.EpochUse
 		use.Unanswered = k.Silent
-		selected = append(selected, selectedEpochs{keyset: k.Name, epochs: k.Retired, use: use, unfinished: CheckRenewed(e.Node, k)})
+		selected = append(selected, selectedEpochs{
+			keyset: k.Name, epochs: k.Retired, use: use, unfinished: CheckRenewed(e.Node, k),
+			endsByDeletion: k.Step == admin.StepWait && slices.ContainsFunc(rows[k.Name], hasDeletion),
+		})
 	}
 	open := func(s selectedEpochs) bool { return len(s.epochs) > 0 || s.unfinished != nil }
 	if !slices.ContainsFunc(selected, open) {

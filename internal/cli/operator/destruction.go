@@ -95,13 +95,7 @@ func (d Destruction) completeOrder(own []admin.KeysetInfo) admin.Erasure {
 // plan returns the epochs that get the order. The receipt has the failures that are known already.
 func (d Destruction) plan(out *KeysetNotes, selected []selectedEpochs) (targets []admin.Target, r Receipt) {
 	for _, s := range selected {
-		plan := EpochPlan{Epochs: s.epochs}
-		if !d.Order.Cancel {
-			guarded := slices.DeleteFunc(slices.Clone(s.epochs), func(epoch uint16) bool { return slices.Contains(s.overridden, epoch) })
-			plan = d.PlanEpochs(s.keyset, guarded, s.use)
-			plan.Epochs = slices.Sorted(slices.Values(slices.Concat(plan.Epochs, s.overridden)))
-		}
-
+		plan := d.planKeyset(s)
 		prefix := "keyset " + s.keyset + ": "
 		if d.Named() {
 			prefix = ""
