@@ -404,11 +404,7 @@ func (l *life) newEpochs(pattern string) {
 
 // destroy schedules destructions, and waits for the end of the short ones. The command may skip a disabled keyset.
 func (l *life) destroy(nodes []string, command string) {
-	var skippable []string
-	for _, word := range l.in(disabled) {
-		skippable = append(skippable, nameOf(word), "the keyset is disabled") // a line about several omits their names
-	}
-	skipped := func(j *job) bool { return j.failedOnly(skippable...) }
+	skipped := func(j *job) bool { return len(l.in(disabled)) > 0 && j.failedOnly("the keyset is disabled") }
 	l.await(commandsWork, func() error {
 		jobs := l.together(nodes, command)
 		for i, j := range jobs {

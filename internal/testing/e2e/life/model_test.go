@@ -25,9 +25,6 @@ type model struct {
 	unattended bool
 	// waiting is set if every member is known to have an unattended wait for each old epoch of overtakenTenant, and there is one.
 	waiting bool
-	// unacknowledged is set if a usage record was lost since the last resize. A reshare then clears the witnesses,
-	// which blocks the wait that would overtake it.
-	unacknowledged bool
 	// threshold is that of the tae3 keysets and of all new ones, and also access_approvals.
 	threshold int
 	// resized says what the last step that grew or shrank the cluster has changed.
@@ -278,11 +275,7 @@ func (m *model) mayResize() bool { return m.suites != onlyTAE1 && m.down == "" }
 
 // orOvertaken adds to each option of a reshare the one in which a wait ends after the proposal.
 func (m *model) orOvertaken(options []string) []string {
-	return slices.Concat(options, m.overtakenReshares(options))
-}
-
-func (m *model) overtakenReshares(options []string) []string {
-	return when(!m.unacknowledged, m.overtaken(options))
+	return slices.Concat(options, m.overtaken(options))
 }
 
 func (m *model) overtaken(options []string) (variants []string) {
@@ -381,7 +374,6 @@ func (m *model) reshare() {
 	before := m.threshold
 	m.threshold = (len(m.nodes) + 1) / 2
 	m.resized.threshold = m.threshold != before
-	m.unacknowledged = false
 	for _, k := range m.keysets {
 		if k.tae3 {
 			k.members = slices.Clone(m.nodes)
@@ -489,7 +481,6 @@ func (m *model) restore(node string, older bool) {
 	for _, k := range m.keysets {
 		k.restored = k.restored || slices.Contains(k.lagging, node)
 	}
-	m.unacknowledged = true
 	delete(m.kept, node)
 	m.outdated, m.beforeEviction = without(m.outdated, node), without(m.beforeEviction, node)
 	m.down = ""
@@ -517,7 +508,6 @@ func (m *model) replace(old string) {
 		k.loseMember(old)
 		k.members = append(without(k.members, old), successor)
 	}
-	m.unacknowledged = true
 	delete(m.owed, old)
 	delete(m.kept, old)
 	m.oweDeletions()

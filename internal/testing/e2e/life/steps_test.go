@@ -229,14 +229,14 @@ var procedures = []procedure{
 		options: func(m *model) []string { // a tae1 keyset would keep min_threshold below that of new tenants
 			return when(m.mayResize() && m.threshold == 2 && m.suites == onlyTAE3, m.orOvertaken(noArguments))
 		},
-		sequels: func(m *model) []string { return m.overtakenReshares(noArguments) },
+		sequels: func(m *model) []string { return m.overtaken(noArguments) },
 		intend: func(m *model, args []string) {
 			m.grow()
 			m.noteOvertaken(args)
 		}},
 	{name: "shrink", weight: 3, risky: true, upsets: true, lasts: 5 * time.Second, unattended: true, perform: (*life).shrink,
 		options: func(m *model) []string { return when(m.mayResize(), m.orOvertaken(m.leavers())) },
-		sequels: func(m *model) []string { return m.overtakenReshares(m.leavers()) },
+		sequels: func(m *model) []string { return m.overtaken(m.leavers()) },
 		intend: func(m *model, args []string) {
 			m.shrink(args[0])
 			m.noteOvertaken(args)

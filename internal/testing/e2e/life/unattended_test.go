@@ -97,7 +97,7 @@ func (l *life) acknowledgeIfAdvised() {
 	acknowledges := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset acknowledge ") }
 	for _, j := range l.together(l.running(), "tae-node doctor --json --dir node") {
 		for _, f := range l.findings(j) {
-			if slices.ContainsFunc(f.Remedies, func(r admin.Remedy) bool { return slices.ContainsFunc(r.Commands, acknowledges) }) {
+			if f.Check != "backup" && slices.ContainsFunc(f.Remedies, func(r admin.Remedy) bool { return slices.ContainsFunc(r.Commands, acknowledges) }) {
 				l.Logf("following the advice: acknowledge; %s", f.Text)
 				l.acknowledge(l.running()...)
 				return
