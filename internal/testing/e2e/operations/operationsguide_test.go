@@ -37,9 +37,6 @@ func followOperationsGuides(t *testing.T, absent string) {
 
 	t.Log("a new keyset")
 	creation := s.Blocks("operations.md", "## Orders by some operators")
-	if absent != "" {
-		creation[0].Text = strings.Replace(creation[0].Text, "--no-wait", s.quote("operations.md", "--suite tae3 --modes sealed,layered")+" --no-wait", 1)
-	}
 	s.operate(creation[0])
 	s.Await("n3", "tae-node keyset list --pending --dir node | grep invoices")
 	s.operate(creation[1])
