@@ -75,13 +75,17 @@ func (m *model) intends(f doctor.JSONFinding) bool {
 	return suspended && onlyUndoes
 }
 
-// findings returns those of a report that the model does not intend.
-func (l *life) findings(j *job) []doctor.JSONFinding {
+func (l *life) allFindings(j *job) []doctor.JSONFinding {
 	var report doctor.JSONReport
 	if err := json.Unmarshal(j.stdout, &report); err != nil {
 		l.require(commandsWork, errors.Join(j.err, fmt.Errorf("got no report: %w", err)))
 	}
-	return slices.DeleteFunc(report.Findings, func(f doctor.JSONFinding) bool { return l.intends(f) || l.describesOutdatedWait(f) })
+	return report.Findings
+}
+
+// findings returns those of a report that the model does not intend.
+func (l *life) findings(j *job) []doctor.JSONFinding {
+	return slices.DeleteFunc(l.allFindings(j), func(f doctor.JSONFinding) bool { return l.intends(f) || l.describesOutdatedWait(f) })
 }
 
 // followDoctors follows the advice of every node, until none has any and all are ready. It reports

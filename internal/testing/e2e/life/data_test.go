@@ -366,15 +366,16 @@ func (l *life) rotateAll([]string) {
 
 // holders returns the nodes that are members of some keyset. The added node's operator looks that up.
 func (l *life) holders() []string {
-	if l.added == "" {
-		return l.nodes
+	if l.added != "" && l.lacksKeys(l.added) {
+		return l.founders()
 	}
-	status, err := l.status(l.added)
+	return l.nodes
+}
+
+func (l *life) lacksKeys(node string) bool {
+	status, err := l.status(node)
 	l.require(commandsWork, err)
-	if slices.ContainsFunc(status.Keysets, admin.Held) {
-		return l.nodes
-	}
-	return l.founders()
+	return !slices.ContainsFunc(status.Keysets, admin.Held)
 }
 
 // newEpochs returns once every member serves a new epoch of the keysets that match a quoted pattern.

@@ -61,6 +61,7 @@ var givenLives = map[string]string{
 	"removal of a node that a keyset never had": "install:tenants:tae3 refresh grow add signup:t3 shrink:n5",
 	"resizing beside a deletion":                "install:tenants:tae3 erase:t2:30d grow grow shrink:n2 cancel:t2",
 	"wait that ends during a reshare":           "install:tenants:tae3:unattended epoch grow:overtaken",
+	"reshare that costs a wait its witnesses":   "install:tenants:tae3:unattended epoch restore:n2:fresh grow:overtaken",
 	"wait that ends during a replacement":       "install:tenants:unattended epoch replace:n4:lost:overtaken",
 	"replacement after a cancelled deletion":    "install:tenants:tae3:following grow erase:t2:30d yearly stop:n2 cancel:t2 replace:n2:lost",
 	"restore of a deleter that lacks an epoch":  "install:orders:tae3:following erase:t1:30d backup:n1 refresh yearly restore:n1:older",
@@ -108,6 +109,7 @@ var costlyLives = []string{
 	"restores during unattended rotation", "restored wait from before a reshare", "restore late in a period", "restored deleter beside an added node",
 	"restart beside a leftover keyset", "outdated share among later members", "deletion that a restore has forgotten",
 	"restore from before a replacement", "shortened wait of a new member", "eviction beside an interrupted wait",
+	"reshare that costs a wait its witnesses",
 }
 
 func TestLife(t *testing.T) {

@@ -96,10 +96,10 @@ func (l *life) passUntil(check func() error) {
 func (l *life) acknowledgeIfAdvised() {
 	acknowledges := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset acknowledge ") }
 	for _, j := range l.together(l.running(), "tae-node doctor --json --dir node") {
-		for _, f := range l.findings(j) {
+		for _, f := range l.allFindings(j) { // a postponed wait is a warning only once it is overdue
 			if f.Check != "backup" && slices.ContainsFunc(f.Remedies, func(r admin.Remedy) bool { return slices.ContainsFunc(r.Commands, acknowledges) }) {
 				l.Logf("following the advice: acknowledge; %s", f.Text)
-				l.acknowledge(l.running()...)
+				l.acknowledge(slices.DeleteFunc(l.running(), l.lacksKeys)...) // a newcomer has nothing to acknowledge yet
 				return
 			}
 		}
