@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -114,7 +115,7 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 		for _, f := range o.findings(j) {
 			remedy, found := o.chooseOn(node, f)
 			found = found && !o.needsNoRemedy(f)
-			id := fmt.Sprint(node, f.Check, remedy)
+			id := findingID(node, f, remedy)
 			if found && o.rounds[id] < maxRounds {
 				due[id] = true
 			}
@@ -127,7 +128,7 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 		}
 		for _, f := range o.findings(o.try(node, command)) {
 			remedy, _ := o.chooseOn(node, f)
-			if id := fmt.Sprint(node, f.Check, remedy); due[id] {
+			if id := findingID(node, f, remedy); due[id] {
 				o.followFinding(node, f, remedy)
 				o.rounds[id]++
 				break
@@ -135,6 +136,13 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 		}
 	}
 	return errors.Join(open...)
+}
+
+var keysetNames = regexp.MustCompile(`\b(orders|tenant-)[\w-]*`)
+
+// findingID leaves out times and counts, but not keysets: after the repair of each, the same remedy may be due again.
+func findingID(node string, f doctor.JSONFinding, remedy admin.Remedy) string {
+	return fmt.Sprint(node, f.Check, keysetNames.FindAllString(f.Text, -1), remedy)
 }
 
 // chooseOn is choose for a node's operator, who also follows doctor's referral to step 3 of "One node is lost" in
