@@ -23,7 +23,7 @@ type selectedEpochs struct {
 	use        admin.EpochUse
 	unfinished error // why destroying them is not enough
 
-	endsByDeletion bool // the eviction's only step here is to wait for the keyset's deletion
+	awaitsDeletion bool
 }
 
 // IsPattern reports whether an argument stands for any number of keysets.
@@ -134,7 +134,6 @@ func (d Destruction) selectExposed(ctx context.Context, own []admin.KeysetInfo) 
 	}
 
 	rows := rowsByName(own)
-	hasDeletion := func(k admin.KeysetInfo) bool { return k.Deletion != nil }
 	for _, k := range e.Keysets {
 		if EndsByDeletion(k, deleted) {
 			cli.Warnf(d.Terminal.Out, "left out %s, which other members have deleted, and whose deletion is scheduled here; "+
@@ -145,7 +144,7 @@ func (d Destruction) selectExposed(ctx context.Context, own []admin.KeysetInfo) 
 		use.Unanswered = k.Silent
 		selected = append(selected, selectedEpochs{
 			keyset: k.Name, epochs: k.Retired, use: use, unfinished: CheckRenewed(e.Node, k),
-			endsByDeletion: k.Step == admin.StepWait && slices.ContainsFunc(rows[k.Name], hasDeletion),
+			awaitsDeletion: awaitsDeletion(k, rows[k.Name]),
 		})
 	}
 	open := func(s selectedEpochs) bool { return len(s.epochs) > 0 || s.unfinished != nil }
@@ -156,6 +155,11 @@ func (d Destruction) selectExposed(ctx context.Context, own []admin.KeysetInfo) 
 		d.leaveRunningWaits(selected, SchedulesOf(own))
 	}
 	return selected, nil
+}
+
+// awaitsDeletion reports whether an eviction's only step is to wait for the keyset's deletion. own has the keyset's entries.
+func awaitsDeletion(k admin.KeysetExposure, own []admin.KeysetInfo) bool {
+	return k.Step == admin.StepWait && slices.ContainsFunc(own, func(e admin.KeysetInfo) bool { return e.Deletion != nil })
 }
 
 func (d Destruction) leaveRunningWaits(selected []selectedEpochs, waits Schedules) {
