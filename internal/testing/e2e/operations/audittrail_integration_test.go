@@ -33,7 +33,6 @@ type trailSite struct {
 	*e2e.OrdersSite
 	script string
 	reads  []servedRead
-	trial  string // the object that `tae-client setup` has read
 }
 
 type servedRead struct {
@@ -60,7 +59,6 @@ func newTrailSite(t *testing.T) *trailSite {
 		s.restart(node)
 	}
 	s.Shell("auditor", "tae-node access export --cluster --dir ../n1/node > cluster.yaml")
-	s.trial = regexp.MustCompile(`(?m) ([0-9a-f]{16})$`).FindStringSubmatch(s.Shell("auditor", "tae-node audit find ../n?/node/audit"))[1]
 	return s
 }
 
@@ -159,7 +157,7 @@ func (s *trailSite) search(code int) (messages string, lacking int) {
 		}
 		delete(nodes, read.object)
 	}
-	if delete(nodes, s.trial); len(nodes) > 0 {
+	if len(nodes) > 0 {
 		s.Errorf("listed, but not served: %v", nodes)
 	}
 	s.Logf("%d reads, %d in periods that are named as lacking\n%s", len(s.reads), lacking, messages)
