@@ -47,6 +47,13 @@ func (l *life) giveClusterFile(machines ...string) {
 	l.runAll(machines, fmt.Sprintf("cp ../%s/next.yaml .\n", operator)+l.page(page, heading, "mv next.yaml"))
 }
 
+// updateKeyMachines follows a change of nodes. A revoked key cannot learn of it, and must still find every quorum.
+func (l *life) updateKeyMachines() {
+	if len(l.keys) > 0 {
+		l.giveClusterFile(l.keyMachines()...)
+	}
+}
+
 // accessFile commits and returns the next version, with the clients of the model.
 func (l *life) accessFile() string {
 	l.serial++

@@ -199,7 +199,5 @@ func (l *life) finishResizing() {
 	l.acknowledge(l.nodes...)
 	l.checkKept()
 	l.keepSchedule()
-	if len(l.keys) > 0 { // as after a replacement
-		l.giveClusterFile(l.keyMachines()...)
-	}
+	l.updateKeyMachines()
 }
