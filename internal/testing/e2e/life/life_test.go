@@ -92,6 +92,7 @@ var givenLives = map[string]string{
 	"shortened wait of a new member":            "install:orders:tae3:following late:n3 erase:t2:30d grow shrink:n2 yearly grow grow shrink:n3 grow",
 	"eviction beside an interrupted wait":       "install:tenants:tae3:following erase:t2:30d yearly yearly grow restore:n2:fresh shrink:n4",
 	"higher threshold after a sign-up":          "install:tenants:tae3 grow add signup:t4 grow",
+	"missed order after two lost records":       "install:tenants:tae3:following backup:n1 restore:n2:fresh yearly restore:n1:older",
 }
 
 // costlyLives are the given lives that wait for .ci/run --full. The others still restore, evict and erase.
@@ -109,7 +110,7 @@ var costlyLives = []string{
 	"restores during unattended rotation", "restored wait from before a reshare", "restore late in a period", "restored deleter beside an added node",
 	"restart beside a leftover keyset", "outdated share among later members", "deletion that a restore has forgotten",
 	"restore from before a replacement", "shortened wait of a new member", "eviction beside an interrupted wait",
-	"reshare that costs a wait its witnesses",
+	"reshare that costs a wait its witnesses", "missed order after two lost records",
 }
 
 func TestLife(t *testing.T) {

@@ -207,10 +207,14 @@ func (l *life) repeatDestructions(node string) {
 	for e, state := range l.erasures(l.nodes) {
 		missed := slices.Contains(state.holders, node) && state.waits[node] == nil
 		if e.number > 0 && missed && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
-			j := l.try(node, e.command()+" --after 30d")
-			if l.standsFor(allEpochs, e) || !j.failedOnly("the keyset is disabled", "to the keyset's deletion") {
-				l.require(commandsWork, j.err)
-			}
+			l.await(commandsWork, func() error {
+				j := l.try(node, e.command()+" --after 30d")
+				l.heedLostRecords(j)
+				if !l.standsFor(allEpochs, e) && j.failedOnly("the keyset is disabled", "to the keyset's deletion") {
+					return nil
+				}
+				return j.err
+			})
 		}
 	}
 }
