@@ -64,6 +64,10 @@ func TestIntegrationShippingWithoutChecksums(t *testing.T) {
 	}
 	s.writeBackups("dir", 1, 2, "needed", "one")
 	ship(0, "", "one")
+	// systemd ignores SIGPIPE, so a command whose reader has ended prints an error.
+	if out := s.shell(fmt.Sprintf("trap '' PIPE; RCLONE_CONFIG=conf %q dir offsite: 2>&1", script)).Expect(0, ""); strings.Contains(out, "Broken pipe") {
+		t.Errorf("a sound shipment prints an error: %s", out)
+	}
 	s.writeBackups("dir", 1, 3, "kept", "two")
 	ship(0, "", "two")
 	s.writeBackups("dir", 1, 4, "kept", "new") // rclone does not say that it has compared sizes only
