@@ -19,7 +19,7 @@ import (
 const hostInventory = `
 tae_nodes:
   hosts:
-    n1: {ansible_host: "fd00::1", private_ip: 10.0.0.1, tae_package: %[1]q, tae_audit_retain_bytes: 8GiB,
+    n1: {ansible_host: "fd00::1", private_ip: 10.0.0.1, tae_package: %[1]q, tae_audit_retain_bytes: 6GiB,
       tae_audit_rclone_config: "{{ inventory_dir }}/n1-audit.conf"}
     n2: {ansible_host: "fd00::2", private_ip: 10.0.0.2, tae_program_source: "{{ inventory_dir }}/bin/tae-node"}
     n3: {ansible_host: "fd00::3", private_ip: 10.0.0.3, tae_package: %[1]q}
@@ -127,7 +127,7 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	}
 	op.run("echo 'my secret' | tae-client --config client.yaml encrypt | tae-client --config client.yaml decrypt; ls /srv/offsite/n[12]/current/manifest", "my secret")
 
-	n1.run("systemctl is-active tae-audit-ship.timer; systemctl start tae-audit-ship; cat /var/lib/tae/node.yaml", "retain_bytes: 8589934592")
+	n1.run("systemctl is-active tae-audit-ship.timer; systemctl start tae-audit-ship; cat /var/lib/tae/node.yaml", "retain_bytes: 6442450944")
 
 	t.Log("a newer program")
 	n.outside(`cp "$1/tae-node" bin/`, e2e.Bin)
@@ -150,9 +150,9 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	})
 	n2.run("tae-node config validate --dir /var/lib/tae; tae-node doctor --dir /var/lib/tae || true", "warn +installed version")
 	n2.keepsNode("the playbook", func() {
-		play(true, "-e", clients, "-e", "{tae_audit_rclone_config: "+n.dir+"/n2-audit.conf, tae_audit_retain_bytes: 8GiB}", "--limit", "n2")
+		play(true, "-e", clients, "-e", "{tae_audit_rclone_config: "+n.dir+"/n2-audit.conf, tae_audit_retain_bytes: 4GiB}", "--limit", "n2")
 	})
-	n2.run("systemctl is-active tae-audit-ship.timer; systemctl start tae-audit-ship; ! grep retain_bytes /var/lib/tae/node.yaml")
+	n2.run("systemctl is-active tae-audit-ship.timer; systemctl start tae-audit-ship; cat /var/lib/tae/node.yaml", "retain_bytes: 8589934592")
 	op.run("ls /srv/offsite/audit/n1/*/audit-* /srv/offsite/audit/n2/*/audit-*")
 	n1.keepsNode("the playbook", func() {
 		out := play(true, "-e", clients, "-e", "tae_upgrade=true", "-e", "{tae_settings: {log_level: debug}}", "--limit", "n1")
