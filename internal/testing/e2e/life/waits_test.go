@@ -49,6 +49,16 @@ type erasure struct {
 
 func (e *erasure) waiting() []string { return slices.Sorted(maps.Keys(e.waits)) }
 
+// vouching counts the running waits that have passed the rule of `keyset destroy`.
+func (e *erasure) vouching() (count int) {
+	for _, wait := range e.waits {
+		if wait.State == admin.DestructionScheduled && !wait.IgnoreStores {
+			count++
+		}
+	}
+	return count
+}
+
 // erasures asks some nodes about every keyset and retired epoch.
 func (l *life) erasures(nodes []string) map[epoch]*erasure {
 	all := map[epoch]*erasure{}
@@ -200,6 +210,7 @@ func (l *life) useDuringWait(args []string) {
 
 // repeatDestructions gives a restored node the orders for retired epochs that the other operators' nodes show.
 // In a suspended keyset, the command may leave an epoch to the deletion, or to a pass once the keyset is enabled.
+// Unless t members' waits vouch for an order, it may need an acknowledgement or a pass.
 func (l *life) repeatDestructions(node string) {
 	if !l.longWaits || node == l.retired.follower {
 		return
@@ -209,11 +220,13 @@ func (l *life) repeatDestructions(node string) {
 		if e.number > 0 && missed && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
 			l.await(commandsWork, func() error {
 				j := l.try(node, e.command()+" --after 30d")
-				l.heedLostRecords(j)
-				if !l.standsFor(allEpochs, e) && j.failedOnly("the keyset is disabled", "to the keyset's deletion") {
-					return nil
+				if state.vouching() < l.threshold && l.heedLostRecords(j) {
+					return j.err
 				}
-				return j.err
+				if l.standsFor(allEpochs, e) || !j.failedOnly("the keyset is disabled", "to the keyset's deletion") {
+					l.require(commandsWork, j.err)
+				}
+				return nil
 			})
 		}
 	}
