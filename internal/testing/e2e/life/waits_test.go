@@ -51,8 +51,9 @@ func (e *erasure) waiting() []string { return slices.Sorted(maps.Keys(e.waits)) 
 
 // vouching counts the running waits that have passed the rule of `keyset destroy`.
 func (e *erasure) vouching() (count int) {
+	running := []admin.DestructionState{admin.DestructionScheduled, admin.DestructionPostponed, admin.DestructionOverdue}
 	for _, wait := range e.waits {
-		if wait.State == admin.DestructionScheduled && !wait.IgnoreStores {
+		if slices.Contains(running, wait.State) && !wait.IgnoreStores {
 			count++
 		}
 	}
